@@ -128,10 +128,8 @@ def test_units_of_the_operator_are_separated(neighbours: tuple[Neighbour, Neighb
         f"sed -i '/Written by zkprov/d' {UNITS}/first.service {UNITS}/second.service; systemctl daemon-reload"
     )
 
-    refused = first.zkprov("upgrade", "--to", NEW, *SWITCH, *ONE_VOTER)
-    refused.expect(3, "shares /opt/zookeeper/current with second.service", "zkprov adopt")
-    first.zkprov("adopt", *QUICK, *ONE_VOTER, timeout_s=300).expect(0)
-    assert links(machine) == {"current": OLD, "current-first": OLD}
+    first.switch("upgrade", NEW)
+    assert links(machine) == {"current": OLD, "current-first": NEW}
 
     # as zkprov 2.0.0 has adopted it
     start = "/var/lib/zkprov-start/first"
@@ -139,6 +137,7 @@ def test_units_of_the_operator_are_separated(neighbours: tuple[Neighbour, Neighb
         f"sed -i s/current-first/current/ {start}/link-jars.sh {UNITS}/first.service.d/zkprov-release.conf;"
         f"ln -sfn /opt/zookeeper/current {start}/current; rm /opt/zookeeper/current-first; systemctl daemon-reload"
     )
+    assert first.after_boot() == OLD
     first.zkprov("plan", "adopt").expect(0)
     first.switch("upgrade", NEW)
     first.zkprov("plan", "adopt").expect(0)

@@ -18,6 +18,7 @@ from zkprov.checks.topology.releases import KEEP_ADMIN_SERVER, TRUST_EMPTY
 from zkprov.checks.topology.static_lists import differs_by_one
 from zkprov.checks.topology.topology import ServerStanding, Topology
 from zkprov.model.cluster.server import ClientAddress, Server, ServerAddress
+from zkprov.model.inventory.adopted_settings import NO_ADMIN_SERVER
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.repair.split_brain import SideServer
@@ -154,6 +155,8 @@ def _forbidden_acts(step: Step, plan: Plan, permits: Permit) -> Iterator[str]:
         yield f"step {step.number} creates a container again, which such a step does not do"
 
     settings = {TRUST_EMPTY, KEEP_ADMIN_SERVER} if step.release else {TRUST_EMPTY}
+    if step.writes_drop_in:
+        settings.add(NO_ADMIN_SERVER)
     if Permit.CHANGE_SECURITY in permits and plan.options.configure:
         settings.update(SWITCHING)
     if step.kind is StepKind.RESTART and not settings.issuperset(step.settings):

@@ -17,6 +17,17 @@ from zkprov.model.release.release import Release
 from zkprov.remote.files.start_paths import drop_in_path
 from zkprov.remote.problem import Command, Problem
 
+_KEEPS_DROP_IN = "/var/lib/zkprov-start/of-2.0"
+"""Stands for a record without `is_returnable`."""
+
+
+def adopt_as_2_0(machine: Machine) -> None:
+    """Gives the operator's unit the drop-in for the release that it runs, as each adoption by zkprov 2.0 did."""
+    add_release(machine, machine.release)
+    machine.files[drop_in_path(machine.host.unit)] = f"# {OURS}\n"
+    machine.files[_record_path(machine)] = f"earlier {machine.release}"
+    machine.files[_KEEPS_DROP_IN] = ""
+
 
 def has_drop_in(machine: Machine) -> bool:
     return drop_in_path(machine.host.unit) in machine.files
@@ -112,10 +123,12 @@ def layout(machine: Machine) -> Layout:
         has_drop_in=adopted,
         whole=adopted,
         former=former if adopted else "",
+        returns_to=former if adopted and _KEEPS_DROP_IN not in machine.files else "",
         releases=machine.releases,
         java=JAVA_MAJOR if machine.server else 0,
         ports=open_ports(machine),
         changed_by=run if adopted else "",
+        problem="" if machine.server or starts_current(machine) else f"no server runs on {machine.host.zoo_cfg}",
     )
 
 

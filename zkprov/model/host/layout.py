@@ -14,6 +14,7 @@ class Layout(msgspec.Struct, frozen=True):
     `has_drop_in`: whether the unit has that drop-in
     `whole`: whether that change is complete; a killed run may have left a part of it
     `former`: the release that the unit starts without the drop-in; empty if unknown
+    `returns_to`: `former`, if a change to that release removes the drop-in; otherwise empty
     `releases`: the releases that are installed in the folder of `current`
     `folder`: where zoo.cfg must move, because the server cannot write next to it or its folder does not last; otherwise empty
     `java`: major version of the Java that runs the server; 0 if unknown
@@ -34,6 +35,7 @@ class Layout(msgspec.Struct, frozen=True):
     has_drop_in: bool = False
     whole: bool = False
     former: str = ""
+    returns_to: str = ""
     releases: tuple[str, ...] = ()
     folder: str = ""
     java: int = 0
@@ -51,3 +53,8 @@ class Layout(msgspec.Struct, frozen=True):
     def suits(self) -> bool:
         """Whether nothing has to change before zkprov can switch releases and change members."""
         return self.switches and not self.folder and not self.outdated and not self.problem
+
+    @property
+    def awaits_takeover(self) -> bool:
+        """Whether the unit starts the operator's jars, and needs only the drop-in to start another release."""
+        return not (self.switches or self.has_drop_in or self.folder or self.problem or self.shared)

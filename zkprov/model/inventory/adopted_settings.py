@@ -12,6 +12,7 @@ WHITELIST = "4lw.commands.whitelist"
 OPENED = ("srvr", "mntr", "conf", "cons", "isro")
 """The four-letter words that an adoption allows."""
 ADMIN_ENABLED = "admin.enableServer"
+NO_ADMIN_SERVER = f"{ADMIN_ENABLED}=false"
 LISTEN_ON_ALL = "quorumListenOnAllIPs"
 
 

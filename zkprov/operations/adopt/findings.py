@@ -25,10 +25,10 @@ from zkprov.model.release.release import Release
 from zkprov.model.security.sasl import FIPS
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.own_line import means_itself
+from zkprov.operations.upgrade.takeover import would_open_admin_server
 
 WORDS = ("srvr", "mntr", "conf", "cons")
 """The four-letter words that a survey uses."""
-DEFAULT_ADMIN_PORT = "8080"
 STAYS_CLOSED = "the server has no AdminServer now, and the new jars would open one"
 REASONS = {
     "reconfigEnabled": "R12: changes of members need it",
@@ -175,7 +175,7 @@ def find_gaps(
             continue
 
         settings = missing_settings(server.id, host, disk, reported_release(facts), _needed_whitelist(facts, disk))
-        if layouts and host.name in layouts and _would_open_admin_server(host, disk, layouts[host.name]):
+        if layouts and host.name in layouts and would_open_admin_server(host, disk, layouts[host.name]):
             settings[ADMIN_ENABLED] = "false"
         if needs_digest and SUPER_DIGEST not in disk.settings:
             settings[SUPER_DIGEST] = HIDDEN
@@ -362,13 +362,6 @@ def _admin_settings(host: InventoryHost, disk: Disk, release: Release | None) ->
     if host.admin_address:
         settings["admin.serverAddress"] = host.admin_address
     return settings
-
-
-def _would_open_admin_server(host: InventoryHost, disk: Disk, layout: Layout) -> bool:
-    """Whether Apache's jars would open a port that is closed now. Debian's jars, and those of 3.4, have no AdminServer."""
-    port = disk.effective.get("admin.serverPort", DEFAULT_ADMIN_PORT).strip()
-    is_closed = bool(layout.ports) and port not in map(str, layout.ports)
-    return not layout.switches and host.admin_port is None and is_closed and _has_admin(disk, None)
 
 
 def _other_reasons_to_restart(facts: ServerFacts, disk: Disk, *, static: bool, is_behind: bool) -> Iterator[str]:

@@ -23,13 +23,13 @@ from zkprov.model.release.release import Release
 from zkprov.operations.adopt.conversion.request import request_conversion
 from zkprov.operations.adopt.findings import find_gaps, member_disks, members_behind
 from zkprov.operations.adopt.layout_plan import member_hosts, repairs_mixed_releases
-from zkprov.operations.adopt.layout_request import read_layouts
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt
 from zkprov.operations.adopt.repair.request import request_repair
 from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
 from zkprov.operations.adopt.stale_inventory import stale_inventory_warnings
 from zkprov.operations.member_arguments import live_members
 from zkprov.operations.restart.releases import accept_running, judge_with_any_release
+from zkprov.operations.upgrade.layout_request import read_layouts
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance

@@ -47,7 +47,6 @@ from zkprov.operations.restart.handler import RollingHandler
 from zkprov.operations.restart.passwords import restart_and_prove
 from zkprov.operations.upgrade.steps import UpgradeHandler, install_releases
 from zkprov.plan.plan import Plan
-from zkprov.plan.restarts import former_release_of
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -133,8 +132,6 @@ class ZooCfgLines(RenderedFiles):
 
     def before_stop(self, run: ActiveRun, health: Health, host: Host, step: Step) -> None:
         check_uses_zoo_cfg(run, health, host, step.server)
-        if step.writes_drop_in:
-            host.layout.note(former_release_of(run.plan, step), run.holder)
 
     def check(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> None:
         host.files.check_replaceable({ZOO_CFG: ""}, run.holder)
@@ -217,7 +214,7 @@ def _why_not_dynamic(health: Health) -> GateResult | None:
 
 
 STEPS = {
-    StepKind.LAY_OUT: StepHandler(partial(install_releases, any_unit=True), nothing_to_undo),
+    StepKind.LAY_OUT: StepHandler(install_releases, nothing_to_undo),
     StepKind.FLAG: StepHandler(write_settings),
     StepKind.RESTART: StepHandler(partial(restart_and_prove, files=ZooCfgLines())),
     StepKind.ADOPT: StepHandler(adopt),

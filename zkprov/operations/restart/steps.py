@@ -76,6 +76,7 @@ from zkprov.operations.restart.static_change import blocker_during_change
 from zkprov.operations.restart.texts import acts_text, change_text, result_text, started_text
 from zkprov.operations.restart.turns import reordered_plan
 from zkprov.operations.start_checks import check_start, read_planned_start
+from zkprov.plan.restarts import former_release_of
 from zkprov.plan.rules.start_checks import PlannedStart, start_of_step
 from zkprov.plan.step import Step
 
@@ -100,7 +101,7 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
 
 
 def _without_changes(step: Step) -> Step:
-    return msgspec.structs.replace(step, files=(), settings=(), release="", reboots=False)
+    return msgspec.structs.replace(step, files=(), settings=(), release="", layout="", reboots=False)
 
 
 def _try_clients(run: ActiveRun, step: Step) -> bool:
@@ -393,6 +394,8 @@ class _Restart:
         if not run.plan.only_starts:
             self._host.service.owe_hook_after_stop()
         self._files.before_stop(run, health, self._host, step)
+        if step.writes_drop_in:
+            self._host.layout.note(former_release_of(run.plan, step), run.holder)
 
         # the next record says that the server may have been stopped
         process = self._instance or process_of(health.topology.survey, step.host)

@@ -28,4 +28,7 @@ def _sync(plan: Plan) -> Command:
     return command.with_options(allow_downgrade=_downgrades(plan), season=season_option(plan), accept=accepted)
 
 
-SYNC = Traits(plain_command=_sync, permits=Permit.SWITCH_RELEASE | Permit.CHANGE_SECURITY)
+SYNC = Traits(
+    plain_command=_sync,
+    permits=Permit.SWITCH_RELEASE | Permit.WRITE_DROP_IN | Permit.REMOVE_DROP_IN | Permit.CHANGE_SECURITY,
+)

@@ -145,7 +145,7 @@ def _switch_release(plan: Plan) -> Command:
 
 UPGRADE = Traits(
     plain_command=_switch_release,
-    permits=Permit.SWITCH_RELEASE,
+    permits=Permit.SWITCH_RELEASE | Permit.WRITE_DROP_IN | Permit.REMOVE_DROP_IN,
     rolls=True,
     fits_later_versions=True,
     # the gate `release` is always needed: an upgrade tells it which releases to allow

@@ -2,7 +2,8 @@
 
 Each release on the upgrade path is installed on all hosts before the first stop. Then one server, an
 observer or a follower, runs it alone for a while. The others follow as in a rolling restart, the
-leader last.
+leader last. If the operator's unit starts the operator's jars, its first restart also gives it zkprov's drop-in. A change
+back to the release of those jars removes it.
 
 `upgrade`, `downgrade` and the rollback of `abort` use the same steps. The plan says which release each
 member may run at each step, which replaces the gate `release` meanwhile.
@@ -33,7 +34,8 @@ from zkprov.checks.topology.releases import (
     why_not_installable,
 )
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED
+from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, NO_ADMIN_SERVER
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import DefinedRelease, Release, concerns
 from zkprov.model.rules import Rule
@@ -41,10 +43,11 @@ from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.operations.draft import Draft
 from zkprov.operations.restart.plan import RestartRequest, RollingRestart, in_restart_order
 from zkprov.operations.upgrade.advice import refuse_mixed, suggest_listing_release, ways_to_get
+from zkprov.operations.upgrade.takeover import notes_about_jars, would_open_admin_server
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AGAIN
-from zkprov.plan.step import Step
+from zkprov.plan.step import CURRENT, FORMER, Step
 from zkprov.plan.step_kinds import StepKind
 
 ReleasePath = tuple[Release, ...] | Blocker
@@ -57,6 +60,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     `target`: the release that all are to run
     `installed`: host → the releases that are installed there completely
     `unswitchable`: host → why it cannot be switched, if it reports that itself
+    `layouts`: host → how its server is started, if zkprov installs its releases
     `defined`: host → the release that a file of the operator chooses, so that zkprov cannot
     `logging`: host → what gives it its logging library; it is read only if the releases come with different ones
     `known`: the releases that all hosts can have
@@ -66,12 +70,21 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     target: Release
     installed: Mapping[str, tuple[str, ...]]
     unswitchable: Mapping[str, str] = {}
+    layouts: Mapping[str, Layout] = {}
     defined: Mapping[str, DefinedRelease] = {}
     logging: Mapping[str, JarsFrom] = {}
     known: frozenset[Release] = frozenset()
 
     def is_installed(self, release: str, host: str) -> bool:
         return release in self.installed.get(host, ())
+
+    def takes_over(self, host: str) -> bool:
+        """Whether the host's unit gets the drop-in."""
+        return host in self.layouts and self.layouts[host].awaits_takeover
+
+    def gives_back(self, host: str, release: Release) -> bool:
+        """Whether the host's unit loses the drop-in, because the operator's own jars are the target."""
+        return release == self.target and host in self.layouts and self.layouts[host].returns_to == str(release)
 
     def path(self, draft: Draft, others: Sequence[Release]) -> ReleasePath:
         """The upgrade path. `others`: the releases that run, without the target."""
@@ -117,7 +130,7 @@ def append_release(draft: Draft, asked: Sequence[Leaver], request: SwitchRequest
 
     (old,) = others
     earlier = len(draft.steps)
-    _append_switches(roll, old, path)
+    _append_switches(roll, old, path, request)
     roll.record()
     draft.notes += _switch_notes(health, old, path, request, draft.steps[earlier:])
     return None
@@ -168,6 +181,9 @@ def _switch_notes(
                 f"{name} lacks {chosen.image}: it is pulled, and its release is checked, before the first stop"
             )
     notes += request.notes(old)
+    notes += notes_about_jars(steps, request.layouts)
+    if closed := ", ".join(step.host for step in steps if NO_ADMIN_SERVER in step.settings):
+        notes.append(f"zoo.cfg gets {NO_ADMIN_SERVER} on {closed}, so that the new jars open no further port")
     edited = ", ".join(step.host for step in steps if KEEP_ADMIN_SERVER in step.settings)
     if edited:
         notes.append(f"zoo.cfg gets {KEEP_ADMIN_SERVER} on {edited}, so that the AdminServer keeps running")
@@ -260,18 +276,27 @@ def _refuse_other_definition(
 
 
 def _refuse_unswitchable(hosts: Sequence[InventoryHost], request: SwitchRequest) -> Blocker | None:
-    reasons = {host.name: host.why_no_switch or request.unswitchable.get(host.name) for host in hosts}
-    evidence = tuple(f"{name}: {why}" for name, why in reasons.items() if why)
+    evidence = []
+    needs_adoption = False
+    for host in hosts:
+        layout = request.layouts.get(host.name, Layout())
+        if host.why_no_switch:
+            evidence.append(f"{host.name}: {host.why_no_switch}")
+        elif host.name in request.unswitchable and not layout.awaits_takeover:
+            obstacle = layout.problem or layout.shared
+            moves = "ZooKeeper cannot write next to its zoo.cfg" if layout.folder else ""
+            evidence.append(f"{host.name}: {obstacle or moves or request.unswitchable[host.name]}")
+            needs_adoption |= not obstacle
     if not evidence:
         return None
     suggestions = []
-    if request.unswitchable:
+    if needs_adoption:
         suggestions.append(Verb.ADOPT.suggest(purpose="lets the units start releases that zkprov can switch"))
     suggestions.append(
         Verb.OK_TO_STOP.suggest(hosts[0].name, purpose="before you change it manually; the same for each member")
     )
     return Blocker(
-        Rule.NONE, "zkprov cannot change the release of every member", evidence=evidence, next=tuple(suggestions)
+        Rule.NONE, "zkprov cannot change the release of every member", evidence=tuple(evidence), next=tuple(suggestions)
     )
 
 
@@ -301,8 +326,11 @@ def _refuse_unavailable(
     releases = [str(release) for release in path]
     suggestions = ways_to_get(releases, hosts[0], inventory, request.command)
 
+    def has(host: InventoryHost, release: str) -> bool:
+        return request.is_installed(release, host.name) or request.gives_back(host.name, Release.parse(release))
+
     def can_have(host: InventoryHost, release: str) -> bool:
-        return host.source_of(release) is not None or request.is_installed(release, host.name)
+        return host.source_of(release) is not None or has(host, release)
 
     if unnamed := [release for release in releases if not any(can_have(host, release) for host in hosts)]:
         named = ", ".join(dict.fromkeys(release for host in hosts for release in host.releases))
@@ -318,7 +346,7 @@ def _refuse_unavailable(
 
     evidence = []
     for host, release in itertools.product(hosts, releases):
-        if not request.is_installed(release, host.name) and (why := why_not_installable(host, release)):
+        if not has(host, release) and (why := why_not_installable(host, release)):
             evidence.append(f"{host.name}: {why}")
     if not evidence:
         return None
@@ -343,7 +371,7 @@ def _refuse_without_rollback(
             continue
         # a sync starts a member that is down before it changes the release, and only while all run the same one
         release = running.get(member.id) or min(running.values())
-        if request.is_installed(str(release), host.name):
+        if request.is_installed(str(release), host.name) or request.takes_over(host.name):
             continue
         evidence.append(f"{host.name} runs {release}, but has no separate installation of it")
         if host.is_local:
@@ -357,14 +385,14 @@ def _refuse_without_rollback(
     return Blocker(Rule.UNDO_WHAT_IS_SURE, "a rollback would be impossible", evidence=tuple(evidence), next=suggestions)
 
 
-def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release]) -> None:
+def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release], request: SwitchRequest) -> None:
     """The installation of each release on the path, then a rolling restart for each."""
     draft = roll.draft
     first = roll.members[0]
-    hosts = tuple(member.host for member in roll.members)
     for release in path:
-        install = draft.next_step(StepKind.LAY_OUT, first.server.id, "", draft.members)
-        draft.append(install, release=str(release), hosts=hosts)
+        if hosts := tuple(member.host for member in roll.members if not request.gives_back(member.host, release)):
+            install = draft.next_step(StepKind.LAY_OUT, first.server.id, "", draft.members)
+            draft.append(install, release=str(release), hosts=hosts)
 
     # if some members run the target already, an earlier run has done the soak
     needs_soak = len(roll.members) >= len(draft.members.servers)
@@ -375,10 +403,22 @@ def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release]
             settings = settings_of_first_start(draft.health, member.host, before, release)
             if ends_admin_server and member.host in without_admin_line(draft):
                 settings += (KEEP_ADMIN_SERVER,)
+            layout = FORMER if request.gives_back(member.host, release) else ""
+            if before == old and request.takes_over(member.host):
+                layout = CURRENT
+                settings += _keep_admin_port_closed(draft, member.host, request.layouts[member.host])
             draft.append(
                 roll.step(member, may_hand_over=may_hand_over),
                 release=str(release),
                 settings=settings,
+                layout=layout,
                 undo=f"start it with {before} again",
             )
             draft.settle(at_least_s=draft.options.soak_s if needs_soak and member is first else 0.0)
+
+
+def _keep_admin_port_closed(draft: Draft, name: str, layout: Layout) -> tuple[str, ...]:
+    host = draft.inventory.host(name)
+    disk = draft.health.topology.survey.disk(name)
+    would_open = host is not None and disk is not None and would_open_admin_server(host, disk, layout)
+    return (NO_ADMIN_SERVER,) if would_open else ()

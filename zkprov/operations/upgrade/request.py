@@ -20,6 +20,7 @@ from zkprov.operations.member_arguments import live_members, members_leaving
 from zkprov.operations.restart.plan import RestartRequest
 from zkprov.operations.restart.releases import judge_with_any_release
 from zkprov.operations.restart.request import with_missing_rights
+from zkprov.operations.upgrade.layout_request import read_layouts
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest
 from zkprov.operations.upgrade.release_switch import SwitchRequest, plan_release_change
 from zkprov.operations.upgrade.steps import installed_releases
@@ -76,7 +77,11 @@ def switch_request(
     """The request to give the members of `restart` this release, with the releases that their hosts have."""
     running = set(running_releases(topology).values())
     installed = installed_releases(ensemble, topology.survey, () if running <= {target} else restart.names)
-    logging = dict.fromkeys(installed.defined, JarsFrom.IMAGE)
+    names = [*installed.unswitchable, *installed.by_host]
+    layouts = read_layouts(ensemble, topology.survey, [ensemble.inventory_host(name) for name in names])
+    taken = {name: layout.releases for name, layout in layouts.items() if layout.awaits_takeover}
+
+    logging = dict.fromkeys(installed.defined, JarsFrom.IMAGE) | dict.fromkeys(taken, JarsFrom.DROP_IN)
     if any(changes_library(release, target) for release in running):
         for name in installed.by_host:
             logging[name] = _logging_jars_from(ensemble, topology.survey, name, target, restart.options)
@@ -86,8 +91,9 @@ def switch_request(
         restart.names,
         no_right=restart.no_right,
         target=target,
-        installed=installed.by_host,
+        installed=installed.by_host | taken,
         unswitchable=installed.unswitchable,
+        layouts=layouts,
         defined=installed.defined,
         logging=logging,
     )

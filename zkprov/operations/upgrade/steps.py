@@ -69,16 +69,13 @@ def installed_releases(ensemble: Ensemble, survey: Survey, names: Sequence[str])
     return installed
 
 
-def install_releases(run: ActiveRun, step: Step, *, any_unit: bool = False) -> str:
-    """Install the release on each host of the step. No server is stopped, and the release stays there after an abort.
-
-    `any_unit`: also if the unit does not start `current` yet
-    """
+def install_releases(run: ActiveRun, step: Step) -> str:
+    """Install the release on each host of the step. No server is stopped, and the release stays there after an abort."""
     run.gates.wait_until_passed()
     hosts = [run.ensemble.host(name) for name in step.hosts]
     most = _installs_at_once(run.ensemble, hosts)
     for first in range(0, len(hosts), most):
-        _install_at_once(run, step, hosts[first : first + most], any_unit=any_unit)
+        _install_at_once(run, step, hosts[first : first + most])
     return f"{step.release} installed on {len(step.hosts)} hosts"
 
 
@@ -92,17 +89,18 @@ def _installs_at_once(ensemble: Ensemble, hosts: Sequence[Host]) -> int:
     return INSTALLS_AT_ONCE
 
 
-def _install_at_once(run: ActiveRun, step: Step, hosts: Sequence[Host], *, any_unit: bool) -> None:
+def _install_at_once(run: ActiveRun, step: Step, hosts: Sequence[Host]) -> None:
     """Returns or raises when all hosts have ended. Only the calling thread uses the ledger."""
     for host in hosts:
         run.raise_if_interrupted()
         take_fence(run, host, step)
         run.events.emit(Acting(what=f"{host.name}: install {step.release}"))
     run.meters.start("installing", hosts[0].name if len(hosts) == 1 else "")
+    getting_drop_in = {other.host for other in run.plan.steps if other.writes_drop_in}
 
     def error_of_install(host: Host) -> ZkprovError | None:
         try:
-            host.releases.install(step.release, run.holder, any_unit=any_unit)
+            host.releases.install(step.release, run.holder, any_unit=host.name in getting_drop_in)
         except ZkprovError as error:
             return error
         return None

@@ -6,6 +6,7 @@ The file `layout` in the control folder records what is needed for both directio
 `start`: the argument of `start_files`; `places`: of the former release
 `folder`: where zoo.cfg has moved; `owner`: of that folder; `rights`: owner and mode of the former file
 `run`: the run that wrote the record
+`is_returnable`: whether a change back to `release` removes the drop-in; an adoption by zkprov 2.0 or older keeps it
 `previous`: the record that this one has replaced, and `moved_again`: whether zoo.cfg moved a second time for it
 `drop_in`, `environment`: in the place of `start`, the texts of a drop-in that has the server's command line
 
@@ -30,7 +31,6 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..links.ports import listeners_beside
 from ..problem import Command, Problem, disk_problem, result_of
 from ..process.fence import check_fence
-from ..process.java import java_of
 from ..process.proc import descriptors_of, executable_of, open_by, owner_of
 from ..process.server_owner import may_write
 from ..process.server_processes import full_path, list_server_commands, unit_of
@@ -41,6 +41,8 @@ from ..secrets.disclosure import passes_password
 from ..software.jar_places import jars_in_folder
 from ..software.releases import has_release, inseparable_from, point_current_to, releases, starts_current
 from ..software.server_software import release_of_jars
+from ..software.shared_link import has_our_command
+from ..software.start_software import java_major_of, release_of_jar, server_jars_of
 from .drop_in_files import start_files
 from .drop_in_setup import describe_start, former_places
 from .moved_zoo_cfg import keep_status_usable, move_zoo_cfg, return_zoo_cfg, undo_second_move
@@ -70,9 +72,10 @@ def look_at_layout(arguments: "Fenced") -> Dict[str, Any]:
         "has_drop_in": has_drop_in,
         "whole": has_drop_in and (linked or not record.get("folder")),
         "former": plain.get("release") or places.get("release") or record.get("release", ""),
+        "returns_to": release_to_return_to(unit, record) if has_drop_in else "",
         "releases": releases(arguments["install_dir"]),
         "folder": "" if linked and folder == linked_folder(arguments) else folder,
-        "java": java_of(executable_of(pid))["major"] if pid else 0,
+        "java": java_major_of(executable_of(pid)) if pid else 0,
         "ports": ports_of(pid) if pid else [],
         "shared": why_not_stopped(arguments["unit"], pid),
         "frozen": has_drop_in and "start" not in record,
@@ -90,6 +93,19 @@ def look_at_layout(arguments: "Fenced") -> Dict[str, Any]:
     layout["hidden"] = [path for path in (start["folder"], *start["files"]) if path]
     layout["copies_command"] = bool(start["command"])
     return layout
+
+
+def release_to_return_to(unit: str, record: Dict[str, Any]) -> str:
+    """The release before the drop-in; empty if its jars are gone, or if the moved zoo.cfg needs the drop-in."""
+    plain = plain_start(unit)
+    if not record.get("is_returnable") or (record["folder"] and not plain.get("folder")):
+        return ""
+    if plain:
+        return str(plain["release"])
+    places = former_places(unit, 0, record["places"])
+    jars = server_jars_of([*places["files"], *([places["folder"] + "/*"] if places["folder"] else [])])
+    is_there_still = jars and release_of_jar(jars[0]) in ("", record["release"])
+    return str(record["release"]) if is_there_still else ""
 
 
 def plain_start(unit: str) -> Dict[str, Any]:
@@ -174,19 +190,24 @@ def new_record(arguments: "Fenced", pid: int, release: str = "", is_new: bool = 
         "owner": [process.st_uid, process.st_gid] if process else record["owner"],
         "rights": record["rights"] if is_linked(arguments) else rights,
         "run": arguments["run"],
+        "is_returnable": bool(record.get("is_returnable")) or not adopted,
         "moved_again": bool(record and folder) and not is_linked(arguments),
     }
 
 
 def check_own_unit(arguments: "Server", pid: int, *, adopted: bool) -> None:
     """Raises `Problem` unless the unit runs this server, and nothing else."""
-    name = arguments["unit"] + ".service"
-    if why_shared(arguments["unit"], pid):
-        raise Problem("unhealthy", why_shared(arguments["unit"], pid), "give ZooKeeper a unit of its own")
+    unit = arguments["unit"]
+    name = unit + ".service"
+    if why_shared(unit, pid):
+        raise Problem("unhealthy", why_shared(unit, pid), "give ZooKeeper a unit of its own")
     if not pid and not adopted:
         raise Problem("unhealthy", f"no server runs on {arguments['zoo_cfg']}", "start the server with its unit")
     if pid and unit_of(pid) != name:
         raise Problem("unhealthy", f"its server was not started by {name}", "correct zkprov_unit, or start it so")
+    if not adopted and has_our_command(unit) and not starts_current(arguments["install_dir"], unit):
+        text = f"zkprov's {name} starts no release in {arguments['install_dir']}"
+        raise Problem("unhealthy", text, "correct zkprov_install_dir")
 
 
 def is_in_place(arguments: "Server", start: Dict[str, Any], pid: int) -> bool:

@@ -35,6 +35,7 @@ class Installation:
             ensemble=SimpleNamespace(host=self._host, hosts=hosts, tasks=THREADS),
             gates=SimpleNamespace(wait_until_passed=lambda: None),
             holder=FenceHolder("4f1c"),
+            plan=SimpleNamespace(steps=()),
             events=UNREAD.events,
             meters=UNREAD,
             raise_if_interrupted=lambda: None,

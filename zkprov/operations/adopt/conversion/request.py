@@ -13,7 +13,7 @@ from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.conversion.plan import ConversionRequest, plan_conversion
-from zkprov.operations.adopt.layout_request import read_layouts
+from zkprov.operations.upgrade.layout_request import read_layouts
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 

@@ -27,7 +27,8 @@ ADDED_FLAG = "-Dadded.later=yes"
 
 def adopt(old: Years) -> None:
     had_admin_server = ":8080 " in old.machines[0].shell("ss -ltn")
-    old.change(*ADOPT, *ALONE).expect(0, "zkprov can change the members", "sees the jars of zkprov")
+    done = old.change(*ADOPT, *ALONE).expect(0, "zkprov can change the members")
+    assert ("sees the jars of zkprov" in done.said) == (old.layout.owner == "root"), "only if zoo.cfg must move"
     assert (":8080 " in old.machines[0].shell("ss -ltn")) == had_admin_server
     assert old.running() == [old.adopted_release]
 

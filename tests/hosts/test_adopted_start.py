@@ -42,7 +42,7 @@ def test_root_gets_nothing_from_the_servers_user(make_machines, tmp_path):
     machine.shell("systemctl daemon-reload")
     restart_by_hand(old)
 
-    old.change(*ADOPT, *ALONE).expect(0)
+    old.change(*UPGRADE).expect(0)
     assert "libmine" not in machine.shell("cat /root/loaded")
     assert "libmine" in machine.shell("cat /proc/$(pgrep java)/maps")
     assert not machine.shell("find /run/zkprov-start /var/lib/zkprov-start ! -user root -o ! -type l -perm /022")
@@ -60,7 +60,7 @@ def test_the_commands_before_a_start_excuse_only_what_they_correct(make_machines
     write(machine, "/srv/zk/jaas.conf", "Server { org.apache.zookeeper.server.auth.DigestLoginModule required; };")
     machine.shell(f"chmod 640 {own} /srv/zk/jaas.conf; systemctl daemon-reload")
     restart_by_hand(old)
-    old.zkprov(*ADOPT, *ALONE, timeout_s=400).expect(0)
+    old.zkprov(*UPGRADE, timeout_s=400).expect(0)
 
     def plan():
         return old.zkprov("plan", "restart", *ALONE, timeout_s=400)
@@ -89,10 +89,9 @@ def test_the_link_moves_and_a_jar_is_added(make_machines, tmp_path):
     old = Years(make_machines, tmp_path, LINKED, 1)
     (machine,) = old.machines
     inside_link = old.made.of(1, zkprov_install_dir="/opt/zookeeper")
-    inside_link(*ADOPT, *ALONE, timeout_s=400).expect(0, "set zkprov_install_dir: /opt/zookeeper-releases")
-    inside_link(*ADOPT, *ALONE).expect(4, "is a link to another release", "--keep-unit")
+    inside_link(*ADOPT, *ALONE, timeout_s=400).expect(0)
+    inside_link(*UPGRADE).expect(3, "is a link to another release", "set zkprov_install_dir: /opt/zookeeper-releases")
     old.made.of(1, zkprov_install_dir="/opt/zookeeper-releases")
-    old.change(*ADOPT, *ALONE).expect(0)
     old.change(*UPGRADE).expect(0, "all run 3.9.7")
 
     machine.shell("""
@@ -117,6 +116,8 @@ def test_adopt_repairs_lost_files_a_replaced_link_and_an_edited_unit(make_machin
     machine.shell("rm /var/lib/zkprov-start/zookeeper/link-jars.sh")
     old.change("restart", *QUICK, *ALONE).expect(4, "link-jars.sh does not exist", "zkprov adopt")
     old.change(*ADOPT, *ALONE).expect(0, "it is written again")
+    machine.shell(f"rm {DROP_IN}; systemctl daemon-reload")
+    old.change(*ADOPT, *ALONE).expect(0, "+ drop-in of the unit")
     old.change(*UPGRADE).expect(0, "all run 3.9.7")
 
     # as a role does that manages zoo.cfg
@@ -148,6 +149,7 @@ def test_the_hidden_jars_do_not_make_up_for_a_damaged_release(make_machines, tmp
     old = Years(make_machines, tmp_path, layout, 1)
     (machine,) = old.machines
     old.change(*ADOPT, *ALONE).expect(0)
+    old.change(*UPGRADE).expect(0, "all run 3.9.7")
     pid = machine.shell("pgrep java")
 
     machine.shell(f"rm {lost}")
@@ -158,7 +160,7 @@ def test_the_hidden_jars_do_not_make_up_for_a_damaged_release(make_machines, tmp
 def test_a_drop_in_with_a_command_line_works_and_is_corrected(make_machines, tmp_path):
     old = Years(make_machines, tmp_path, ROLE, 1)
     (machine,) = old.machines
-    old.change(*ADOPT, *ALONE).expect(0)
+    old.adopt_as_2_0(*ALONE)
     freeze_command_line(machine)
     restart_by_hand(old)
     old.change(*UPGRADE).expect(0, "all run 3.9.7")

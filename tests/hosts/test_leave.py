@@ -40,9 +40,11 @@ def test_an_adopted_and_upgraded_server_keeps_its_release(make_machines, tmp_pat
     assert "version=3.9.7" in machine.shell(f"cat {LOG}")
     old.zkprov("check", "--timeout", "20").expect(0, "1 of 1 members can start again")
 
-    old.zkprov(*ADOPT, *ALONE, timeout_s=400).expect(0, "sees the jars of zkprov")
+    old.zkprov(*ADOPT, *ALONE, timeout_s=400).expect(0)
     old.zkprov(*ADOPT, *ALONE).expect(0, "nothing to do")
-    # the state before this adoption is that after the leave
+    downgrade = ("downgrade", "--to", old.adopted_release, "--soak", "0s", *QUICK, *ALONE)
+    old.zkprov(*downgrade, timeout_s=400).expect(0, "zkprov mounts its jars")
+    # the state before this takeover is that after the leave
     old.zkprov("adopt", "--revert", "--no-backup", *QUICK, *ALONE, timeout_s=400).expect(0)
     assert old.running() == ["3.9.7"]
     leave(old.zkprov, old.machines)
@@ -52,7 +54,7 @@ def test_own_jars_stay_and_timers_go(make_machines, tmp_path):
     old = Years(make_machines, tmp_path, ROLE, 1)
     (machine,) = old.machines
     machine.shell(f"cp {ROLE.home}/lib/commons-io-*.jar {ROLE.home}/lib/our-login-1.0.jar")
-    old.zkprov(*ADOPT, *ALONE, timeout_s=400).expect(0)
+    old.adopt_as_2_0(*ALONE)
     ensemble = old.zkprov("status", "-o", "json").json["ensemble"]["name"]
     files = schedule.systemd(f"patch-{ensemble}", ["/bin/true", "-E", ensemble, "--scheduled"], "/", "root")
     for name, text in files.items():

@@ -94,6 +94,15 @@ class Years:
             assert not unplanned, f"{machine.name}: {unplanned}\n{done}"
         return done
 
+    def adopt_as_2_0(self, *options: str) -> None:
+        """Leaves the drop-in for the same release, and a record without `is_returnable`, as each adoption by 2.0 did."""
+        switch = ("--no-backup", "--soak", "0s", *QUICK, *options)
+        self.zkprov(*ADOPT, *options, timeout_s=400).expect(0)
+        self.zkprov("upgrade", "--to", "3.9.7", *switch, timeout_s=400).expect(0)
+        for machine in self.machines[: self.size]:
+            machine.shell(f"""sed -i 's/"is_returnable": true, //' /var/lib/zkprov/{machine.name}/layout""")
+        self.zkprov("downgrade", "--to", self.adopted_release, "--reason", "2.0", *switch, timeout_s=400).expect(0)
+
     def seen(self) -> list[dict[str, tuple[object, ...]]]:
         """What lies in the folders that packages, scripts and roles fill."""
         return [files_of(m, "/etc", "/opt", "/usr/share/zookeeper") for m in self.machines[: self.size]]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from tests.simulation.edges.host_releases import adopt_as_2_0
 from tests.simulation.support.scene import Scene
 from tests.simulation.world.unit import unit_path
 from zkprov.model.config.jvm_flags import IGNORE_UNKNOWN, LOG_INFO
@@ -40,6 +41,8 @@ def with_flag_in_place_of_line(scene: Scene, key: str, flag: str) -> None:
 @pytest.mark.parametrize("release", ["3.9.5", "3.8.6"])
 def test_a_prepared_host_runs_the_release_of_the_members_and_is_upgraded(release: str) -> None:
     scene = Scene("healthy 3", "release 3.8.6", "spare zk4", OWN_UNITS, ADOPT)
+    for member in members_of(scene):
+        adopt_as_2_0(member)
     new = scene["zk4"]
     new.files[unit_path(new.host)] = own_unit = scene["zk1"].files[unit_path(new.host)]
     new.release = release
@@ -51,7 +54,7 @@ def test_a_prepared_host_runs_the_release_of_the_members_and_is_upgraded(release
 
 
 def test_a_prepared_host_gets_no_drop_in_if_the_members_have_none() -> None:
-    scene = Scene("healthy 3", "spare zk4", OWN_UNITS, f"{ADOPT} --keep-unit")
+    scene = Scene("healthy 3", "spare zk4", OWN_UNITS, ADOPT)
     new = scene["zk4"]
     new.files[unit_path(new.host)] = scene["zk1"].files[unit_path(new.host)]
     assert scene.play("add zk4").exit_code == 0

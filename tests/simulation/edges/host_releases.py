@@ -49,7 +49,7 @@ def check_switchable(machine: Machine) -> None:
         folder = machine.host.install_dir
         text = f"{unit}.service does not start the release in {folder}/current, so zkprov cannot switch it"
         remedy = "correct zkprov_unit or zkprov_install_dir"
-        raise Problem("fixed", text, remedy, [Command("adopt", "changes the unit instead")])
+        raise Problem("fixed", text, remedy)
 
 
 def linked_release(machine: Machine) -> str:

@@ -22,6 +22,8 @@ def _change(name: str, before: str, command: str, servers: str, exit_code: int =
     return Change(name, tuple(before.split("; ")), command, tuple(servers.split()), exit_code)
 
 
+_OWN_JARS = "healthy 3; release 3.8.6; own unit zk1, zk3"
+"""zk2 has zkprov's unit, as a server that was added after the adoption."""
 _ON_OWN_LAYOUT = (
     _change("add", "healthy 3; spare zk4", "add zk4", "zk1 zk3 zk4"),
     _change("add-second", "healthy 1; spare zk2", "add zk2", "zk1 zk2"),
@@ -45,10 +47,17 @@ _ON_OWN_LAYOUT = (
     _change("upgrade", "healthy 3; release 3.8.6", "zkprov upgrade --to 3.9.5 --soak 1s", "zk1 zk2 zk3"),
     _change("downgrade", "healthy 3", "zkprov downgrade --to 3.8.6 --soak 1s --reason bug", "zk1 zk2 zk3"),
     _change("adopt", "static 3", "zkprov adopt --soak 1s", "zk1 zk2 zk3"),
-    _change("adopt-unit", "static 3; own unit zk1, zk2, zk3", "zkprov adopt --soak 1s", "zk1 zk2 zk3"),
+    _change("adopt-unit", "static 3; release 3.8.0; own unit zk1, zk2, zk3", "zkprov adopt --soak 1s", "zk1 zk2 zk3"),
+    _change("upgrade-unit", _OWN_JARS, "zkprov upgrade --to 3.9.5 --soak 1s", "zk1 zk2 zk3"),
+    _change(
+        "downgrade-unit",
+        f"{_OWN_JARS}; zkprov upgrade --to 3.9.5 --soak 1s",
+        "zkprov downgrade --to 3.8.6 --soak 1s --reason bug",
+        "zk1 zk2 zk3",
+    ),
     _change(
         "revert",
-        "healthy 3; own unit zk1, zk2, zk3; zkprov adopt --soak 1s",
+        "healthy 3; release 3.8.0; own unit zk1, zk2, zk3; zkprov adopt --soak 1s",
         "zkprov adopt --revert",
         "zk1 zk2 zk3",
     ),

@@ -58,7 +58,7 @@ FAULTS = {
 }
 """An ensemble → its faults, and the commands that are played after each of them."""
 
-ADOPTED = ("healthy 3", "own unit zk1, zk2, zk3", "zkprov adopt --soak 1s")
+ADOPTED = ("healthy 3", "release 3.8.0", "own unit zk1, zk2, zk3", "zkprov adopt --soak 1s")
 FURTHER = {
     (*HOSTS, "slow disk zk1 0.002s"): (*VERDICTS, *STOPS, "add zk4", "add --all-missing --dry-run"),
     FIVE_HOSTS: REMOVALS[::2],

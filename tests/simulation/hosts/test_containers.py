@@ -7,8 +7,9 @@ import pytest
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.checked_play import play_checked
 
-# scenarios/containers.txt has the changes that need an edit of the Compose file, and containers have no unit to revert
+# scenarios/containers.txt has the changes that need an edit of the Compose file, and containers have no unit to change
 OTHERWISE = ("upgrade", "upgrade-static", "downgrade", "sync-release", "revert")
+OTHERWISE += ("adopt-unit", "upgrade-unit", "downgrade-unit")
 # `--same-host` empties no container, and refills no container of a static ensemble
 REFUSED = ("replace-data", "replace-data-static", "replace-disk-static")
 

@@ -11,7 +11,7 @@ from zkprov.operations import capacity
 
 OLDER = ("healthy 3", "release 3.8.6")
 WITH_SPARE = ("healthy 3", "spare zk4")
-NOT_ADOPTED = ("healthy 3", "own unit zk1, zk2, zk3")
+NOT_ADOPTED = ("healthy 3", "release 3.8.0", "own unit zk1, zk2, zk3")
 
 
 @pytest.mark.parametrize(

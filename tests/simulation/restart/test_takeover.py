@@ -7,6 +7,7 @@ import pytest
 from tests.simulation.edges import host_releases
 from tests.simulation.edges.host_releases import adopt_as_2_0, has_drop_in
 from tests.simulation.support.scene import Scene
+from tests.simulation.world.build import inventory_host
 from zkprov.model.host.layout import Layout
 from zkprov.plan.step_kinds import StepKind
 
@@ -30,6 +31,46 @@ def with_own_jars(own: list[str] = ALL, setup: str = "healthy 3", release: str =
 
 def mounted(scene: Scene) -> list[str]:
     return [name for name, machine in scene.world.machines.items() if has_drop_in(machine)]
+
+
+@pytest.mark.parametrize("setup", ["static 3", "standalone"])
+def test_an_adoption_leaves_the_jars(setup):
+    scene = with_own_jars(ALL[: 1 if setup == "standalone" else 3], setup)
+    outcome = scene.play("zkprov adopt")
+    assert outcome.exit_code == 0, outcome.text
+    assert not mounted(scene) and not any(step.release for step in outcome.plan.steps)
+    assert scene.play("zkprov adopt").plan is None and scene.last.exit_code == 0
+    assert scene.play("zkprov plan sync --detailed-exitcode").exit_code == 0, scene.last.text
+
+
+def test_a_new_server_needs_the_archive_that_the_adoption_did_not():
+    scene = Scene("static 3", "spare zk4", f"release {OLD}", "own unit zk1, zk2, zk3", "zkprov adopt", checked=False)
+    listed = scene["zk4"].host
+    scene["zk4"].releases = ()
+    scene.set_variables("zk4", releases={}, archive="")
+    refused = scene.play("add zk4")
+    assert refused.exit_code != 0 and not scene.acts and "archive" in refused.text
+    scene["zk4"].host = listed
+    assert scene.play("add zk4", "wait 16m", UPGRADE).exit_code == 0
+    assert scene.releases == [NEW] * 4 and mounted(scene) == ALL
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ("crash zk1", "wipe zk1", "wait 5s", "replace zk1 --same-host"),
+        ("wipe zk1, zk2", "wait 5s", "zkprov recover --wiped zk1=disk --wiped zk2=disk"),
+    ],
+    ids=["replace", "recover"],
+)
+def test_a_repair_asks_for_the_archive_before_it_acts(lines):
+    scene = with_own_jars(setup="static 3")
+    refused = scene.play("zkprov adopt", *lines)
+    assert refused.exit_code == 4 and not scene.acts and "archive" in refused.text
+    for name in ALL:
+        scene.set_variables(name, releases=inventory_host(1, OLD).releases)
+    assert scene.play(lines[-1]).exit_code == 0, scene.last.text
+    assert scene.releases[0] == OLD
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ _options = with_options(
     click.option(
         "--keep-unit",
         is_flag=True,
-        help="Leave units and releases as they are; `upgrade` may then refuse.",
+        help="Leave units and releases as they are, even if the adoption is then refused.",
     ),
     duration_option(
         "--soak",
@@ -63,8 +63,8 @@ _definition = ChangeDefinition(
     run_help=(
         "zkprov shows the plan, asks for confirmation and runs it. It adds missing settings to zoo.cfg of every member and "
         "leaves the other lines as they are. Then it restarts the members one at a time, the leader last.\n\n"
-        "If the release is too old, or the unit starts a fixed one, zkprov installs a release next to it and lets the unit start "
-        "that. `--revert` returns to the former units and releases.\n\n"
+        "Units and jars stay as they are. Only if the release is too old, or zoo.cfg must move, zkprov installs a release and "
+        "lets the unit start that. `--revert` returns to the former units and releases.\n\n"
         "The members stay the same. A static configuration becomes a dynamic one.\n\n"
         "If another tool has overwritten zoo.cfg since the adoption, this command repairs that first.\n\n"
         "A standalone server becomes an ensemble of one, to which add-node can add servers. Its restart is a short outage.\n\n"

@@ -55,6 +55,12 @@ class Layout(msgspec.Struct, frozen=True):
         return self.switches and not self.folder and not self.outdated and not self.problem
 
     @property
+    def needs_adoption(self) -> bool:
+        """Whether zoo.cfg must move, or zkprov's change of the start needs a repair. Also if that is unknown."""
+        is_changed = self.moved or self.has_drop_in or not self.is_read
+        return bool(self.folder) or (is_changed and not self.suits)
+
+    @property
     def awaits_takeover(self) -> bool:
         """Whether the unit starts the operator's jars, and needs only the drop-in to start another release."""
         return not (self.switches or self.has_drop_in or self.folder or self.problem or self.shared)

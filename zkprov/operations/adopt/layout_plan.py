@@ -1,7 +1,7 @@
-"""Decides which release an adoption installs, and which units and config folders it changes, so that later upgrades work.
+"""Decides which release an adoption installs, and which units and config folders it changes. Usually it changes none.
 
-A release that is too old for changes of members is replaced by the nearest one that is new enough. Otherwise the present release is
-installed again, next to the old files, and the unit starts that one.
+A release that is too old for changes of members is replaced by the nearest one that is new enough. If zoo.cfg must move, the unit
+needs the drop-in too, and the present release is installed again. Any other unit keeps its jars until the first upgrade.
 """
 
 from __future__ import annotations
@@ -131,14 +131,18 @@ def _find_need(
     if mixed and (keep_unit or not repairs_mixed_releases(topology, layouts)):
         return None
 
-    unsuited = {host.name: layouts[host.name] for host in hosts if not layouts[host.name].suits}
+    upgrades = not mixed and not min(running.values()).allows_membership_changes
+    unsuited = {
+        host.name: layout
+        for host in hosts
+        if (layout := layouts[host.name]).needs_adoption or (upgrades and not layout.suits)
+    }
     of_unsuited = [running[name] for name in unsuited if name in running]
     old = of_unsuited[0] if of_unsuited else min(running.values())
     # while releases differ, each member keeps its own one, and `upgrade` can then bring them together
     unsuited = {name: layout for name, layout in unsuited.items() if running.get(name, old) == old}
     if unsuited and keep_unit:
         return None
-    upgrades = not old.allows_membership_changes and not mixed
     if not unsuited and not upgrades:
         return None
 
@@ -191,7 +195,7 @@ def repairs_mixed_releases(topology: Topology, layouts: Mapping[str, Layout]) ->
     """Whether an adoption accepts different releases, because `upgrade` cannot end that before a unit is repaired."""
     is_dynamic = topology.live is not None and bool(topology.live.version)
     names = [facts.name for facts in topology.members]
-    return is_dynamic and all(name in layouts for name in names) and any(not layouts[name].suits for name in names)
+    return is_dynamic and all(name in layouts for name in names) and any(layouts[name].needs_adoption for name in names)
 
 
 def _refuse_shared_units(layouts: Mapping[str, Layout]) -> Blocker | None:

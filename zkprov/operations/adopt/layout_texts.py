@@ -14,6 +14,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release, concerns
 from zkprov.model.suggestion import Verb
 from zkprov.operations.adopt.findings import group_by_text
+from zkprov.operations.upgrade.takeover import CONSEQUENCES
 from zkprov.plan.difference import Difference
 
 REVERT = Verb.ADOPT.command(revert=True)
@@ -66,6 +67,8 @@ def notes_about(
     on_hosts = {host.name: _notes_on(moves[host.name]) for host in hosts if host.name in moves}
     notes = list(group_by_text(on_hosts))
 
+    if taken := ", ".join(name for name, layout in moves.items() if not layout.has_drop_in):
+        notes.append(f"{taken}: zkprov mounts its jars over yours; {CONSEQUENCES}")
     stay = "the old release and unit stay"
     if moves and old.has_reconfig:
         notes.append(f"{stay}; to go back: {REVERT}")

@@ -1,4 +1,4 @@
-"""`zkprov_releases` of a new inventory: the archives that `adopt` and new servers need. Their checksums are left empty."""
+"""`zkprov_releases` of a new inventory: the archives that new servers and some adoptions need. Their checksums are left empty."""
 
 from __future__ import annotations
 
@@ -27,6 +27,6 @@ def release_entries(releases: Iterable[Release]) -> dict[str, dict[str, str]]:
 
 
 def missing_checksum(release: Release) -> Gap:
-    what = f"the sha512 of {release} in zkprov_releases, which adopt and new servers need"
+    what = f"the sha512 of {release} in zkprov_releases, which new servers and some adoptions need"
     how = f"name a local archive if the hosts cannot download it. Copy the sha512 from {ARCHIVE.format(release)}.sha512"
     return Gap((), what, how)

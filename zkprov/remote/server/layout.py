@@ -41,7 +41,7 @@ from ..secrets.disclosure import passes_password
 from ..software.jar_places import jars_in_folder
 from ..software.releases import has_release, inseparable_from, point_current_to, releases, starts_current
 from ..software.server_software import release_of_jars
-from ..software.shared_link import has_our_command
+from ..software.shared_link import adopted_link, has_our_command
 from ..software.start_software import java_major_of, release_of_jar, server_jars_of
 from .drop_in_files import start_files
 from .drop_in_setup import describe_start, former_places
@@ -68,7 +68,8 @@ def look_at_layout(arguments: "Fenced") -> Dict[str, Any]:
     install_dir, unit = arguments["install_dir"], arguments["unit"]
     layout: Dict[str, Any] = {
         "switches": starts_current(install_dir, unit) and not inseparable_from(install_dir, unit),
-        "moved": has_drop_in or (linked and not plain.get("folder")),
+        # the link shows a drop-in that has been deleted
+        "moved": has_drop_in or bool(adopted_link(unit)) or (linked and not plain.get("folder")),
         "has_drop_in": has_drop_in,
         "whole": has_drop_in and (linked or not record.get("folder")),
         "former": plain.get("release") or places.get("release") or record.get("release", ""),

@@ -103,11 +103,12 @@ def check_starts_current(install_dir: str, unit: str) -> None:
         link = release_link(install_dir, unit)
         text = f"{unit}.service does not start the release in {link}, so zkprov cannot switch it"
         remedy = "correct zkprov_unit or zkprov_install_dir"
-        raise Problem("fixed", text, remedy, [Command("adopt", "changes the unit instead")])
+        repair = [Command("adopt", "writes its drop-in again")] if adopted_link(unit) else []
+        raise Problem("fixed", text, remedy, repair)
 
 
 def inseparable_from(install_dir: str, unit: str) -> "List[str]":
-    """`sharing_servers`, if the operator's own command names the link. Only an adoption separates such a unit."""
+    """`sharing_servers`, if the operator's own command names the link. Only the drop-in separates such a unit."""
     return [] if adopted_link(unit) or has_our_command(unit) else sharing_servers(install_dir, unit)
 
 

@@ -43,7 +43,7 @@ from ..software.unit_command import (
     unit_variables,
 )
 from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
-from .mounted_jars import classpath_with_release, reaches_mount, replace_release
+from .mounted_jars import advice_for_list, classpath_with_release, listed_jars, reaches_mount, replace_release
 from .options import words_of
 from .preparation import UNLESS_PREPARED, Preparation
 
@@ -229,7 +229,15 @@ class StartCommand:
             self.switch_release(start, unit)
         if has_mounts or self.mounts_release:
             self.check_own_classpath(unit)
+        if self.wanted["release"] and (self.mounts_release or self.wanted["as_before_adoption"]):
+            self.check_list_of_jars()
         return start
+
+    def check_list_of_jars(self) -> None:
+        """This needs no installed release, so that a plan shows it."""
+        listed = listed_jars(self.own_start.classpath)
+        if listed and self.own_start.complete:
+            self.add_obstacle("files", "the jars of another release have other names; " + advice_for_list(listed))
 
     def check_own_classpath(self, unit: str) -> None:
         """A drop-in only replaces jars, so the unit's own classpath must still lead to them."""

@@ -50,12 +50,41 @@ def library_of(name: str) -> str:
     return re.sub(r"(-[0-9].*)?\.jar\Z", "", name)
 
 
+def listed_jars(classpath: "list[str]") -> "list[str]":
+    """The entries that name single jars of the release's folder, and so find only jars of these names in its mount.
+
+    Empty if all jars of a release reach the classpath: by a wildcard, or by the manifest of a mounted jar.
+    """
+    places = jar_places(classpath)
+    if not places or places["files"]:
+        return []
+    folder = os.path.realpath(places["folder"])
+    entries = [entry for entry in classpath if os.path.realpath(os.path.dirname(entry)) == folder]
+    return [] if any(entry.endswith("/*") for entry in entries) else entries
+
+
+def why_list_fails(listed: "list[str]", jars: "list[str]") -> str:
+    """Names the first of the `listed_jars` that a start with `jars` lacks, and the remedy; empty if it has all."""
+    seen = set(map(os.path.basename, jars))
+    for entry in listed:
+        if os.path.basename(entry) not in seen and os.path.isfile(entry):
+            return f"the mount of its drop-in hides {entry}; {advice_for_list(listed)}"
+    return ""
+
+
+def advice_for_list(listed: "list[str]") -> str:
+    return f"in its classpath, write {os.path.dirname(listed[0])}/* in the place of the single jars"
+
+
 def replace_release(classpath: "list[str]", jars: "list[str]") -> "list[str]":
     """The classpath with `jars` in the place of its release, or in front if it has none."""
     places = jar_places(classpath)
     if not places:
         return jars + classpath
     folder = places["folder"] and os.path.realpath(places["folder"])
+    listed = set(map(os.path.basename, listed_jars(classpath)))
+    if listed:
+        jars = [jar for jar in jars if os.path.basename(jar) in listed]
 
     def is_hidden(jar: str) -> bool:
         return os.path.realpath(jar) in places["files"] or os.path.realpath(os.path.dirname(jar)) == folder

@@ -46,6 +46,7 @@ from .command import StartCommand
 from .data import read_data
 from .data_settings import read_data_settings
 from .logins import LoginFiles, account_of_user, uses_kerberos, why_unreadable
+from .mounted_jars import listed_jars, why_list_fails
 from .options import LEFT_OUT, for_trial, limiting_options, log_places, running_options, start_time
 from .preparation import UNLESS_PREPARED
 from .stopped_user import account_of_start
@@ -217,6 +218,7 @@ class StartSurvey(StartCommand):
             self.add_unknown("its trial fails{}: {}".format(UNLESS_PREPARED, why))
         else:
             causes = [why_closed(jar, MAY_READ, trial.account) for jar in jars if jar in closed]
+            causes += filter(None, [why_list_fails(listed_jars(self.own_start.classpath), jars)])
             self.add_obstacle("trial", with_likely_cause(why, causes, jars))
 
     def files_of_trial(self) -> "Dict[str, bytes]":

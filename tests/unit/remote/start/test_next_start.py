@@ -240,6 +240,39 @@ def test_mounted_jars_do_not_help_a_classpath_without_zookeeper(host, monkeypatc
     assert obstacles(host, facts) == [f"jars: ZooKeeper's jar is not in {classpath}"]
 
 
+def with_list(host: Host, snappy: str) -> str:
+    """A unit whose classpath names each jar. zkprov's release has snappy 1.1."""
+    host.write("opt/current/lib/snappy-1.1.jar")
+    host.write(f"zk/lib/snappy-{snappy}.jar")
+    listed = ":".join(map(str, sorted((host.root / "zk/lib").iterdir())))
+    return BY_CURRENT.replace("ROOT/opt/current/lib/*", listed)
+
+
+@pytest.mark.parametrize("release", ["3.9.5", "3.9.7"], ids=["installed", "not installed"])
+@pytest.mark.parametrize("has_drop_in", [True, False])
+def test_a_list_of_jars_gets_no_other_release(host, monkeypatch, has_drop_in, release) -> None:
+    if has_drop_in:
+        mount_current(host, monkeypatch)
+    change = {} if has_drop_in else {"as_before_adoption": True, "gets_drop_in": True}
+    facts = read(host, with_list(host, "1.1"), release=release, **change)
+    (obstacle,) = (text for text in obstacles(host, facts) if text.startswith("files: "))
+    assert "write ROOT/zk/lib/* in the place" in obstacle
+    assert read(host, BY_SCRIPT, release="3.9.5", **change).obstacles == ()
+
+
+@pytest.mark.usefixtures("server_port")
+@pytest.mark.parametrize("snappy", ["1.1", "1.2"])
+def test_a_trial_with_a_list_gets_only_the_listed_names(host, monkeypatch, snappy) -> None:
+    mount_current(host, monkeypatch)
+    host.write("path/java", FAKE_JAVA.replace("*Removed*)", "*snappy*) ;; *)"))
+    facts = read(host, with_list(host, snappy))
+    if snappy == "1.1":
+        assert facts.obstacles == () and "ROOT/opt/current/lib/snappy-1.1.jar" in classpath_of_trial(host)
+    else:
+        (obstacle,) = obstacles(host, facts)
+        assert "hides ROOT/zk/lib/snappy-1.2.jar; in its classpath, write ROOT/zk/lib/*" in obstacle
+
+
 def test_an_adopted_unit_does_not_need_the_jars_that_its_mount_hides(host, monkeypatch) -> None:
     mount_current(host, monkeypatch)
     (host.root / "zk/lib/zookeeper-3.8.6.jar").unlink()

@@ -31,6 +31,10 @@ def warnings_about_start(name: str, start: StartFacts) -> Iterator[Evidence]:
         line = f"$nrconf{{override_rc}}{{'^{unit}$'}}=0;"
         remedy = f"write `{line}` into /etc/needrestart/conf.d/{unit}.conf"
         yield Evidence(name, f"needrestart restarts it after updates, without a check of the quorum; {remedy}")
+    if jars := start.replaced_jars:
+        named = ", ".join(jars[:2]) + (f" and {len(jars) - 2} more" if jars[2:] else "")
+        remedy = "see `zkprov help start/adopt patch-a-library`"
+        yield Evidence(name, f"does not use your {named}, because zkprov mounts its own jars there; {remedy}")
 
     if limits := start.limits or start.unchanged_limits:
         heap = heap_by(limits.next, limits.memory_kb) or 0

@@ -144,6 +144,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     `same_jar`: whether the running server has that file open
     `listeners`: those of the host; none if no server is seen to run
     `outdated_drop_in`: whether the drop-in of `zkprov adopt` has a command line, or no longer suits the unit
+    `replaced_jars`: the operator's jars that have changed beneath the mounts of that drop-in
     `has_own_network`: whether it starts in a new network namespace, in which no other program has its ports
     `recreation`: as in `Disk`, and also for a host without any files; None if it was not read, or there is no container
     `limits`: None unless they differ from those of a running server; otherwise `unchanged_limits` has them
@@ -177,6 +178,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     flags: tuple[tuple[str, ...], tuple[str, ...]] | None = None
     unchanged_limits: JavaLimits | None = None
     supervision: Supervision = Supervision()
+    replaced_jars: tuple[str, ...] = ()
 
 
 class StartChange(msgspec.Struct, frozen=True):

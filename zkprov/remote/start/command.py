@@ -46,6 +46,7 @@ from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_s
 from .mounted_jars import advice_for_list, classpath_with_release, listed_jars, reaches_mount, replace_release
 from .options import words_of
 from .preparation import UNLESS_PREPARED, Preparation
+from .replaced_jars import replaced_jars
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -132,6 +133,8 @@ class StartCommand:
             lib = os.path.dirname(start.classpath[0])
             mounted_jar = "" if self.wanted["as_before_adoption"] else start_folder(self.unit) + "/current.jar"
             start.classpath = classpath_with_release(self.own_start, lib, mounted_jar)
+            if not self.wanted["release"]:
+                self.facts["replaced_jars"] = replaced_jars(self.unit, self.own_start.classpath, lib)
 
     def flags_of(self, word: str) -> "List[str]":
         """The word, or the flags that its file will have."""

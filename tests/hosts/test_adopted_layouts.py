@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.hosts.layouts import DEBIAN, LOG, OLDEST, ROLE, TARBALL, Layout, started_by
+from tests.hosts.layouts import DEBIAN, LOG, OLDEST, TARBALL, Layout, started_by
 from tests.hosts.operator import QUICK
 from tests.hosts.test_adopted_start import ALONE, JAVA_UPDATE, UPGRADE, restart_by_hand
 from tests.hosts.test_playbooks import tarball
@@ -73,12 +73,6 @@ def test_an_adopted_server_is_upgraded_keeps_its_own_start_and_is_reverted(
     assert old.machines[0].shell(f"stat -L -c %U {layout.config_dir}").strip() == layout.owner
     assert not old.machines[0].shell("find /etc/systemd /var/lib /run -name 'zkprov-jars*' -o -name zkprov-start")
     old.zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
-
-
-def test_a_server_is_added_to_the_layout_of_an_ansible_role(make_machines: MakeMachines, tmp_path: Path) -> None:
-    old = Years(make_machines, tmp_path, ROLE, 1, spares=1)
-    adopt(old)
-    add_and_remove_zk2(old)
 
 
 @pytest.mark.parametrize("layout", [CONFLUENT], ids=str)

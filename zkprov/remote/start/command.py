@@ -206,10 +206,11 @@ class StartCommand:
     def start_by_unit(self, unit: str) -> "Optional[JavaStart]":
         self.unit = unit
         own_settings = unit_settings(unit, without=RELEASE_DROP_INS)
+        texts = planned_drop_in(unit, self.planned)
         if self.wanted["as_before_adoption"]:
-            self.settings = unit_settings(unit, without=[RELEASE_DROP_IN], also=[parked_drop_in_path(unit)])
+            parked = [parked_drop_in_path(unit)]
+            self.settings = unit_settings(unit, without=[RELEASE_DROP_IN], also=parked, texts=texts)
         else:
-            texts = planned_drop_in(unit, self.planned)
             self.settings = unit_settings(unit, planned=self.planned.get("unit", ""), texts=texts)
         self.preparation = Preparation(unit, self.settings)
         self.has_own_mounts = any(own_settings.get(key) for key in (*MOUNT_SETTINGS, "RootDirectory", "RootImage"))

@@ -20,9 +20,12 @@ __all__ = ["files", "host", "server_port"]
 
 
 @pytest.mark.usefixtures("server_port")
-def test_a_flag_that_java_rejects_is_found_before_the_stop(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "change", [{}, {"release": "3.9.5", "as_before_adoption": True, "gets_drop_in": True}], ids=["restart", "takeover"]
+)
+def test_a_flag_that_java_rejects_is_found_before_the_stop(host: Host, monkeypatch: pytest.MonkeyPatch, change) -> None:
     monkeypatch.setattr(start_paths, "UNIT_FOLDER", str(host.root / "etc"))
-    (obstacle,) = obstacles(host, read(host, BY_SCRIPT, files=((JAVA_DROP_IN, "-XX:+Removed"),)))
+    (obstacle,) = obstacles(host, read(host, BY_SCRIPT, files=((JAVA_DROP_IN, "-XX:+Removed"),), **change))
     assert "Unrecognized VM option 'Removed'" in obstacle
 
 

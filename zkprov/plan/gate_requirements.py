@@ -65,7 +65,10 @@ def _needs_from(whole: Plan, step: Step, number: int, traits: Traits) -> Needs:
 
 def _allowed_releases(plan: Plan, number: int) -> dict[int, frozenset[str]] | None:
     if switches_release(plan):
-        return {server_id: frozenset({release}) for server_id, release in releases_before(plan, number).items()}
+        # an adoption may have moved the restart of a stuck member before one that had begun
+        begun = {step.server: step.release for step in plan.steps_from(number + 1) if step.begun and step.release}
+        before = releases_before(plan, number)
+        return {server: frozenset({release, begun.get(server, release)}) for server, release in before.items()}
     planned = frozenset(plan.releases.values())
     changes_members = plan.joiners or plan.leavers or plan.kind == PlanKind.NEW_DISK
     if len(planned) > 1 and changes_members:

@@ -105,8 +105,10 @@ def completion(commands: Sequence[Ended]) -> Ended | None:
         own_runs |= runs
         if outcome.result is not None and outcome.result.state is State.UNDONE:
             # `add-node` continues a rebuild whose addition was undone
-            verb = "add-node" if change.name in REBUILDS else change.name
-            advised = [words for words in map(pasted_words, outcome.suggestions) if words[:1] == [verb]]
+            verbs = ["add-node"] if change.name in REBUILDS else [change.name]
+            if change.name == "replace-node":
+                verbs.append("remove-node")  # the new server has joined
+            advised = [words for words in map(pasted_words, outcome.suggestions) if words and words[0] in verbs]
             repetitions.update(map(with_usual_options, advised[-1:]))
     return None
 

@@ -39,8 +39,10 @@ def started_options(server: ServerCommand, reads_files: bool = True) -> "list[st
 def with_variables(arguments: "list[str]", environment: str) -> "list[str]":
     """Adds the options that Java takes from its variables. `environment`: as in /proc."""
     variables = variables_in(environment)
-    options = _words(variables.get("JAVA_TOOL_OPTIONS", "")) + _words(variables.get("JDK_JAVA_OPTIONS", ""))
-    options += arguments + _words(variables.get("_JAVA_OPTIONS", ""))
+    options = options_in_variable(variables.get("JAVA_TOOL_OPTIONS", "")) + options_in_variable(
+        variables.get("JDK_JAVA_OPTIONS", "")
+    )
+    options += arguments + options_in_variable(variables.get("_JAVA_OPTIONS", ""))
     return [re.sub(r"\A-XX:VMOptionsFile=", "@", option) for option in options]
 
 
@@ -75,10 +77,10 @@ def expanded(word: str) -> "list[str]":
 
 
 def options_in_file(text: str) -> "list[str]":
-    return _words(re.sub("(" + _QUOTED + ")|#.*", r"\1", text))
+    return options_in_variable(re.sub("(" + _QUOTED + ")|#.*", r"\1", text))
 
 
-def _words(text: str) -> "list[str]":
+def options_in_variable(text: str) -> "list[str]":
     words = re.finditer("(?:" + _QUOTED + r"|\S)+", text)
     return [re.sub(_QUOTED, r"\1\2", word.group()) for word in words]
 

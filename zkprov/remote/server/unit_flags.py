@@ -10,7 +10,14 @@ import re
 from ..files.file_changes import make_folders, remove_file
 from ..files.records import OURS, write
 from ..files.start_paths import flags_drop_in_path
-from ..process.java_options import IGNORE_UNKNOWN, expanded, lacking_flags, meaning_of
+from ..process.java_options import (
+    IGNORE_UNKNOWN,
+    expanded,
+    lacking_flags,
+    meaning_of,
+    options_in_file,
+    options_in_variable,
+)
 from ..process.systemd import systemctl
 from ..secrets.disclosure import passes_password, public_flag
 from ..shell.words import UNKNOWN
@@ -31,6 +38,8 @@ HEAD = """\
 MARK = "# From zkprov_heap and zkprov_jvm_flags. zkprov sync replaces the next two lines.\n"
 SECTION = re.compile(r"\n?" + re.escape(MARK) + r".*\n.*\n?")
 COLLECTOR = re.compile(r"-XX:\+Use(Serial|Parallel|ParallelOld|ParNew|ConcMarkSweep|G1|Z|Shenandoah)GC")
+OF_VARIABLE = re.compile(r"-(X|D|agent|javaagent|verbose|enable|disable|[ed]s?a\b|-[\w-]+=)")
+"""Java rejects the options of its launcher there, such as `-server`."""
 
 
 def variable_in(settings: "Dict[str, List[str]]") -> "List[str]":
@@ -38,14 +47,19 @@ def variable_in(settings: "Dict[str, List[str]]") -> "List[str]":
     present = ""
     for line in settings.get("Environment", []):
         present = unit_variables(line).get(VARIABLE, present)
-    return present.split()
+    return options_in_variable(present)
 
 
 def lines_that_add(settings: "Dict[str, List[str]]", flags: "Sequence[str]") -> str:
     """What the unit has in the variable already stays before the new flags."""
-    value = " ".join([*variable_in(settings), *(flag.replace("%", "%%") for flag in flags)])
+    value = " ".join(map(_as_one_option, [*variable_in(settings), *(flag.replace("%", "%%") for flag in flags)]))
     quoted = re.sub(r'(["\\])', r"\\\1", value)
     return f'[Service]\nEnvironment="{VARIABLE}={quoted}"\n'
+
+
+def _as_one_option(flag: str) -> str:
+    quote = '"' if "'" in flag else "'"
+    return quote + flag + quote if re.search(r"""[\s"']""", flag) else flag
 
 
 def options_by(unit: str, settings: "Dict[str, List[str]]") -> "Optional[List[str]]":
@@ -61,7 +75,7 @@ def flags_to_add(asked: "Sequence[str]", own: "Optional[List[str]]", section: st
 
     `own`: the unit's options; None if unknown. `section`: the present one
     """
-    added = lacking_flags(asked, own or [])
+    added = [flag for flag in lacking_flags(asked, own or []) if OF_VARIABLE.match(flag)]
     if own is None:
         # an agent that the unit has too would start twice
         added = [flag for flag in added if meaning_of(flag)[0] != flag or flag.replace("%", "%%") in section]
@@ -91,6 +105,7 @@ def planned_text(unit: str, asked: "Sequence[str]") -> str:
     own_file = text_of(fragment_of(unit)) if fragment_of(unit) else OURS
     if OURS in own_file:
         return text
+    asked = options_in_file("\n".join(asked))
     if "jvm_flags" in own_file:
         asked = [flag for flag in asked if flag.startswith("-Xmx")]
     rest = SECTION.sub("", text)
@@ -109,7 +124,8 @@ def planned_drop_in(unit: str, files: "Dict[str, str]") -> "Dict[str, str]":
 def compare_unit_flags(unit: str, asked: "Sequence[str]", running: "Optional[List[str]]") -> "Dict[str, Any]":
     """The fields of `UnitFlags`. `running`: the options of the server; None if none runs."""
     text = present_text(unit)
-    if MARK not in text and not lacking_flags(asked, running or []):
+    options = options_in_file("\n".join(asked))
+    if MARK not in text and not lacking_flags(options, running or []):
         return {}
     now, then = settings_with(unit, text), settings_with(unit, planned_text(unit, asked))
     before, after = options_by(unit, now), options_by(unit, then)
@@ -117,7 +133,7 @@ def compare_unit_flags(unit: str, asked: "Sequence[str]", running: "Optional[Lis
         old, new = ([flag.replace("%%", "%") for flag in variable_in(settings)] for settings in (now, then))
         own = [option for option in running or [] if option not in old]
         before, after = own + old, own + new
-    return describe_change(asked, before, after)
+    return describe_change(options, before, after)
 
 
 def describe_change(asked: "Sequence[str]", before: "List[str]", after: "List[str]") -> "Dict[str, Any]":
@@ -132,8 +148,11 @@ def describe_change(asked: "Sequence[str]", before: "List[str]", after: "List[st
 def write_drop_in(path: str, text: str) -> None:
     """Removes it if the text is empty. systemd must read its units again."""
     if text:
-        make_folders(os.path.dirname(path), 0o755)
-        write(path, text.encode(), 0o600 if passes_password(text) else 0o644)
+        folder = os.path.dirname(path)
+        make_folders(folder, 0o755)
+        # the text repeats what the unit has in the variable, which may come from a private file
+        repeats_unit = variable_in(settings_with(os.path.basename(folder)[: -len(".service.d")], ""))
+        write(path, text.encode(), 0o600 if repeats_unit or passes_password(text) else 0o644)
     elif os.path.exists(path):
         remove_file(path)
 

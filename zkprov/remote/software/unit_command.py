@@ -6,6 +6,7 @@ ZooKeeper's user may control the scripts that name them, so the paths must not b
 import os
 import re
 
+from ..process.java_options import options_in_variable
 from ..shell.trace import SERVER_CLASS, find_program, java_calls, script_text
 from ..shell.words import UNKNOWN, file_test, matching_files
 from .unit_files import logical_lines, service_name, unit_settings
@@ -123,7 +124,7 @@ def start_of_call(words: "List[str]", environment: "Dict[str, str]") -> JavaStar
         start.java = words[0]
         start.java_path = java_path
     start.needs = files_named_by(options)
-    first, second, last = (environment.get(name, "").split() for name in OPTION_VARIABLES)
+    first, second, last = (options_in_variable(environment.get(name, "")) for name in OPTION_VARIABLES)
     start.options = first + second + options + last
     start.environment = {name: value for name, value in environment.items() if UNKNOWN not in value}
     return start

@@ -122,6 +122,29 @@ def test_a_unit_that_overrides_the_variable_gets_no_flag(host: Host, file: str) 
     assert compare_unit_flags("zk", ["-Xmx384m"], ["-Xmx200m"]) == {"old": [], "new": [], "given": []}
 
 
+@pytest.mark.parametrize("flag", ["-server", "--add-opens java.base/java.lang=ALL-UNNAMED"])
+def test_an_option_of_the_launcher_is_not_given(host: Host, flag: str) -> None:
+    host.start(DIRECT)
+    assert planned_text("zk", [flag]) == ""
+    assert compare_unit_flags("zk", [flag], ["-Xmx256m"])["given"] == []
+
+
+def test_a_quoted_flag_stays_one_flag(host: Host) -> None:
+    host.start(DIRECT)
+    asked, started = '-XX:OnOutOfMemoryError="kill -9 %p"', "-XX:OnOutOfMemoryError=kill -9 %p"
+    assert change([asked], ["-Xmx256m", started]) == ([], [])
+    assert change([asked], ["-Xmx256m"]) == ([], [started])
+    apply(host, asked)
+    assert change([asked], ["-Xmx256m", started]) == ([], [])
+    assert unit_flags.options_by("zk", unit_flags.unit_settings("zk"))[-1] == started
+
+
+def test_each_value_of_the_unit_s_variable_stays_private(host: Host, drop_in: Path) -> None:
+    host.start(DIRECT, "Environment=_JAVA_OPTIONS=-Dapi.key=1")
+    apply(host, "-Xmx384m")
+    assert drop_in.stat().st_mode & 0o777 == 0o600
+
+
 def test_a_password_in_the_unit_s_variable_stays_private(host: Host, drop_in: Path) -> None:
     host.start(DIRECT, "Environment=_JAVA_OPTIONS=-Dssl.keyStore.password=first")
     apply(host, "-Xmx384m")

@@ -140,7 +140,6 @@ class Executor(ActiveRun):
         self._prepared: set[int] = set()
         """The servers for which this attempt has run the hook before their removal."""
         self.ensemble.on_play = self._on_play_event
-        self.ensemble.is_patch_run = self.plan.options.reboot
 
     @property
     def handler(self) -> Handler:

@@ -189,6 +189,7 @@ class PlanRun(BaseRun):
         """The plan with all its steps, as the journal and the ledger have it."""
         self.ensemble.connect_string = connect_string(plan, self.ensemble.inventory.hosts)
         self.ensemble.tunnels.new_hosts.update(joiner.host for joiner in plan.joiners)
+        self.ensemble.is_patch_run = plan.options.reboot
         self._number_in_part = 1
         self.journal = context.journal
         self.who = context.who

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Iterator, Mapping
 from functools import cache, partial
 
@@ -62,5 +63,5 @@ def _libraries_of_archive(ensemble: Ensemble, path: str) -> Mapping[str, str] | 
     try:
         with open_file(path) as file, tarfile.open(fileobj=file) as archive:
             return libraries_in(archive.getnames())
-    except (OSError, EOFError, tarfile.TarError):
+    except (OSError, EOFError, tarfile.TarError, zlib.error):
         return None

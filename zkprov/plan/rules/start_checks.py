@@ -234,7 +234,8 @@ def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict])
 def waivable_obstacles(failed: Mapping[PlannedStart, StartVerdict]) -> Iterator[Blocker]:
     for word, parts in ((NEXT_START, READ_FROM_HOST), (OTHER_RELEASE, (StartPart.RELEASE,))):
         if lines := _obstacle_lines({start: verdict.only(*parts) for start, verdict in failed.items()}):
-            yield Blocker(Rule.ASK_EVERY_SERVER, "the check of the next start", lines, waived_by=(word,))
+            waiver = Waiver(f"add --accept {word}", word)
+            yield Blocker(Rule.ASK_EVERY_SERVER, "the check of the next start", lines, (waiver,), waived_by=(word,))
 
 
 def _obstacle_lines(verdicts: Mapping[PlannedStart, StartVerdict]) -> tuple[str, ...]:

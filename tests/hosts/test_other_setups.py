@@ -142,4 +142,4 @@ def test_the_layout_of_an_ansible_role_is_healthy_and_adoption_can_be_planned(
     """The link to the installed release belongs to ZooKeeper's user."""
     made = set_up(ROLE)
     is_healthy(made.zkprov)
-    made.zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.7 and new zoo.cfg")
+    made.zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with new zoo.cfg")

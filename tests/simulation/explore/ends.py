@@ -139,8 +139,8 @@ def _allowed_after_faults(end: End, hit: Collection[str], command: str) -> Allow
         "the server and the backup on a host that a fault has hit": lambda difference: (
             difference.aspect in (Aspect.SERVER, Aspect.BACKUP) and difference.host in hit
         ),
-        "the setting that a refill writes for one start, if a fault has started that server again": lambda difference: (
-            difference.name == "db.autocreate" and difference.host in hit and command == "replace-node"
+        "the setting that a refill writes for one start, if a fault or its repair has started the server": lambda difference: (
+            difference.name == "db.autocreate" and bool(hit) and command == "replace-node"
         ),
         "the hosts of a rebuild, which plans again without one that a fault has hit": lambda difference: (
             bool(hit) and command in REBUILDS and difference.aspect in (Aspect.MEMBER, Aspect.SERVER, Aspect.BACKUP)

@@ -144,7 +144,7 @@ def test_an_undone_run_suggests_the_role_that_overrides_the_inventory() -> None:
     scene = Scene(*THREE, "break start zk4")
     scene["zk4"].host = replace(scene["zk4"].host, role=Role.OBSERVER)
     scene.play("add zk4 --role participant")
-    assert suggestion_lines(scene.last.result.next)[-1] == "zkprov add-node zk4 --role participant"
+    assert suggestion_lines(scene.last.result.next)[-1] == "zkprov add-node zk4 --role participant --settle 1s"
 
 
 def test_abort_waits_until_a_new_voter_serves_and_records_it() -> None:

@@ -520,7 +520,7 @@ class TestLeaderStoppedForAnElection:
 
     def test_abort_says_how_to_move_its_data_aside_once_it_is_removed(self) -> None:
         scene = Scene(*self.SETUP, self.REMOVE, "at before disable zk3: kill", "wait 15s", "abort")
-        assert scene.last.commands == ("remove-node zk3",)
+        assert scene.last.commands == ("remove-node zk3 --no-backup --override R4 --reason x --step-timeout 5s",)
 
     def test_a_signal_in_the_next_step_does_not_call_the_new_observer_stopped(self) -> None:
         scene = Scene(*self.SETUP, self.DEMOTE, "before step 2: interrupt")

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.ends import (
+    REBUILDS,
     Ended,
     can_sync,
     check_none_is_down,
@@ -129,8 +130,11 @@ class CheckedPlayer(Player):
         if wanted.end is None or done is None or done.end is None:
             return "not done"
         faults = self.stage.faults[wanted.earlier_faults :]
-        check_same_end(wanted.end, done.end, hit_hosts(self.stage.faults, faults), change.name)
         world = self.stage.world
+        hit = hit_hosts(self.stage.faults, faults)
+        if change.name in REBUILDS:
+            hit |= world.hosts_of_failed_hooks - done.end.members.keys()
+        check_same_end(wanted.end, done.end, hit, change.name)
         # after the many faults of servers, a plan for each scenario would take too long
         is_in_doubt = not faults or bool(world.hooks) or next_starts(world) != wanted.next_starts
         if is_in_doubt and can_sync(world, wanted.end):

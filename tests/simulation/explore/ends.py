@@ -143,7 +143,9 @@ def _allowed_after_faults(end: End, hit: Collection[str], command: str) -> Allow
             difference.name == "db.autocreate" and bool(hit) and command == "replace-node"
         ),
         "the hosts of a rebuild, which plans again without one that a fault has hit": lambda difference: (
-            bool(hit) and command in REBUILDS and difference.aspect in (Aspect.MEMBER, Aspect.SERVER, Aspect.BACKUP)
+            bool(hit)
+            and command in REBUILDS
+            and difference.aspect in (Aspect.MEMBER, Aspect.SERVER, Aspect.BACKUP, Aspect.HOOK)
         ),
         "the hooks of a refill, if a new plan finds the disk empty, and configures the host": lambda difference: (
             "-refill" in difference.name and HookRun("after-configure", difference.host, server_runs=False) in end.hooks

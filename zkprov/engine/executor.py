@@ -207,20 +207,22 @@ class Executor(ActiveRun):
         if removal is not None:
             self._prepare_removal(removal, step)
         if removal is None or step.kind is not StepKind.REMOVE:
-            self.dependents.after_hook(step, has_run=self._run_hook("before", step))
+            self.dependents.after_hook(step, has_run=self._run_hook_of_step("before", step))
         summary = self.handler.for_step(step).act(self, step)
         self.leader_watch.end()
-        self._run_hook_after(step)
+        self._run_hook_of_step("after", step)
         self.dependents.after(step)
         return StepReport(summary, longest_pause_s=emit_write_pauses(self))
 
-    def _run_hook_after(self, step: Step) -> None:
+    def _run_hook_of_step(self, when: Literal["before", "after"], step: Step) -> bool:
         try:
-            self._run_hook("after", step)
+            return self._run_hook(when, step)
         except NotHealthyError as error:
-            if step.kind is not StepKind.RESTART or step.release or not (step.files or step.settings):
+            has_restarted = when == "after" and step.kind is StepKind.RESTART
+            keeps_files = has_restarted and not step.release and (step.files or step.settings)
+            if not keeps_files and step.kind is not StepKind.SEASON:
                 raise
-            # the server keeps its new files, so a new plan would leave it out, and its hook too
+            # no undo takes back new files or the time of a wait, so a new plan would leave out this hook
             raise InterruptedRun(str(error), remedy=suggestions_then(error, RESUME, ABORT)) from None
 
     def _prepare_removal(self, removal: Step, step: Step) -> None:

@@ -100,7 +100,7 @@ class HostConnection:
             raise InterruptedRun(f"interrupted in the hook {name}", place=self._name, remedy=RESUME)
         if failure := world.hook_failure:
             world.hook_failure = None
-            world.hosts_of_failed_hooks.add(self._name)
+            world.failed_hooks[name] = self._name
             self._process.spend(failure.takes_s)
             raise NotHealthyError(f"the hook {name} {failure.problem}", place=self._name, remedy=f"fix the hook {name}")
         world.succeeded_hooks.append((name, self._name, machine.server is not None))

@@ -48,6 +48,7 @@ from tests.simulation.language.views import view
 from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.oracle import live_config
 from tests.support.same_end import End
+from zkprov.plan.run_state import State
 
 VIOLATED = "VIOLATED: "
 RUN = "RUN"
@@ -132,9 +133,12 @@ class CheckedPlayer(Player):
         faults = self.stage.faults[wanted.earlier_faults :]
         world = self.stage.world
         hit = hit_hosts(self.stage.faults, faults)
+        is_planned_again = any(
+            one.outcome.result and one.outcome.result.state is State.UNDONE for one in commands
+        ) and "-season" not in " ".join(world.failed_hooks)
         if change.name in REBUILDS:
-            hit |= world.hosts_of_failed_hooks - done.end.members.keys()
-        check_same_end(wanted.end, done.end, hit, change.name)
+            hit |= set(world.failed_hooks.values()) - done.end.members.keys()
+        check_same_end(wanted.end, done.end, hit, change.name, is_planned_again=is_planned_again)
         # after the many faults of servers, a plan for each scenario would take too long
         is_in_doubt = not faults or bool(world.hooks) or next_starts(world) != wanted.next_starts
         if is_in_doubt and can_sync(world, wanted.end):

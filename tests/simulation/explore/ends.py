@@ -125,16 +125,22 @@ def hit_hosts(faults: Sequence[Fault], since_change: Sequence[Fault]) -> set[str
     return {name for fault in (*since_change, *returned) for name in fault.servers}
 
 
-def check_same_end(undisturbed: End, disturbed: End, hit: Collection[str] = (), command: str = "") -> None:
+def check_same_end(
+    undisturbed: End, disturbed: End, hit: Collection[str] = (), command: str = "", *, is_planned_again: bool = False
+) -> None:
     """`hit`: the hosts that a fault has hit. `command`: the name of the change. Raises `Violation`."""
     for hook, host, server_runs in misplaced_hooks(undisturbed):
         state = "running" if server_runs else "stopped"
         raise Violation(Promise.SAME_END, f"without a fault, {hook} runs only beside the {state} server of {host}")
-    if found := differences(undisturbed, disturbed, {**ALLOWED, **_allowed_after_faults(disturbed, hit, command)}):
+    if found := differences(
+        undisturbed,
+        disturbed,
+        {**ALLOWED, **_allowed_after_faults(disturbed, hit, command, is_planned_again=is_planned_again)},
+    ):
         raise Violation(Promise.SAME_END, str(found[0]))
 
 
-def _allowed_after_faults(end: End, hit: Collection[str], command: str) -> Allowed:
+def _allowed_after_faults(end: End, hit: Collection[str], command: str, *, is_planned_again: bool) -> Allowed:
     return {
         "the server and the backup on a host that a fault has hit": lambda difference: (
             difference.aspect in (Aspect.SERVER, Aspect.BACKUP) and difference.host in hit
@@ -146,6 +152,9 @@ def _allowed_after_faults(end: End, hit: Collection[str], command: str) -> Allow
             bool(hit)
             and command in REBUILDS
             and difference.aspect in (Aspect.MEMBER, Aspect.SERVER, Aspect.BACKUP, Aspect.HOOK)
+        ),
+        "the hooks of the newcomer period, if a new plan waits for a voter that the former one has added": lambda difference: (
+            "-season" in difference.name and is_planned_again
         ),
         "the hooks of a refill, if a new plan finds the disk empty, and configures the host": lambda difference: (
             "-refill" in difference.name and HookRun("after-configure", difference.host, server_runs=False) in end.hooks

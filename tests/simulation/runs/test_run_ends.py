@@ -457,7 +457,7 @@ def test_an_undone_run_that_cannot_read_the_members_says_so(scene: Scene) -> Non
 def test_a_slow_joiner_is_added_again_with_a_longer_limit(scene: Scene) -> None:
     scene.play("slow sync zk4 15s", ADD)
     *advice, again = suggestion_lines(result_of(scene, State.UNDONE, 4).next)
-    assert again == "zkprov add-node zk4 --step-timeout 1m"
+    assert again == "zkprov add-node zk4 --step-timeout 1m --settle 1s"
     assert advice and not any("--step-timeout" in line for line in advice)
 
 

@@ -69,7 +69,8 @@ class World:
         """The name of each, its host, and whether the server of that host was running."""
         self.interrupted_hooks: list[str] = []
         """Those that a signal has ended."""
-        self.hosts_of_failed_hooks: set[str] = set()
+        self.failed_hooks: dict[str, str] = {}
+        """Name → host."""
         self.hook_failure: HookFailure | None = None
         """How the next hook ends."""
         self.files_at_start: dict[str, dict[str, str]] = {}

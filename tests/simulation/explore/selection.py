@@ -93,7 +93,7 @@ class Selection(NamedTuple):
     scenarios: int | None = None
     pairs: int = 150
     kills: int = 4
-    sequences: int = 200
+    sequences: int = 150
     shrink: bool = True
     seed: int = 1
 

@@ -136,7 +136,7 @@ def test_a_failed_first_step_has_changed_nothing() -> None:
 @pytest.mark.parametrize("role", ["", " --role observer"])
 def test_an_undone_run_suggests_the_joiners_that_are_left(role: str) -> None:
     scene = Scene("healthy 3", "spare zk4, zk5, zk6", "break start zk5", f"add zk4 zk5 zk6{role}")
-    assert suggestion_lines(scene.last.result.next)[-1] == f"zkprov add-node zk5 zk6{role}"
+    assert suggestion_lines(scene.last.result.next)[-1] == f"zkprov add-node zk5 zk6{role} --settle 1s"
     assert "as before" not in scene.last.result.stands
 
 

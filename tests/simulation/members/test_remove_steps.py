@@ -268,7 +268,7 @@ class TestAbort:
         scene = Scene("healthy 4", REMOVE, "at after reconfig: kill", *crash, "wait 10s", "abort")
         assert (retired(scene).id, retired(scene).fate) == (1, LEFT_BEHIND)
         assert "zk1 is no longer a member" in scene.last.result.stands
-        assert scene.last.commands == (("remove-node zk1",) if is_running else ())
+        assert scene.last.commands == (("remove-node zk1 --no-backup --step-timeout 5s",) if is_running else ())
 
     def test_keeps_the_record_of_the_run(self) -> None:
         scene = Scene("healthy 4", REMOVE, "at before set-aside zk1: kill", "wait 10s")

@@ -100,7 +100,7 @@ def test_a_server_that_the_quorum_needs_starts_before_the_hook_after_its_reboot(
 def test_the_result_does_not_advise_to_start_the_server_that_the_undo_has_started() -> None:
     scene = scene_with("before-reboot")
     result = scene.play("restart zk1 --reboot", "at after hook before-reboot zk1: crash zk2").result
-    assert suggestion_lines(result.next)[0] == "zkprov restart --only zk2    starts it"
+    assert suggestion_lines(result.next)[0] == "zkprov restart --only zk2 --settle 1s    starts it"
 
 
 def test_a_rescue_runs_the_hook_before_the_start_if_the_one_after_the_stop_has_run():

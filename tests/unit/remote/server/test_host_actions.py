@@ -334,7 +334,7 @@ def test_a_restart_runs_the_operator_s_hooks(
     put(host.config_dir, {"zoo.cfg": "x"})
     systemd.acts("inactive")
     ran: list[str] = []
-    monkeypatch.setattr("zkprov.hosts.ssh.host_plays.has_hook", lambda _, name: name == "after-stop")
+    monkeypatch.setattr(plays_of(remote), "has_hook", lambda name: name == "after-stop")
     monkeypatch.setattr(plays_of(remote), "hooks", lambda when, part, *_: ran.append(f"{when}-{part}"))
     remote.service.restart(0.1)
     assert systemd.asked == ["stop", "reset-failed", "start"]

@@ -30,6 +30,7 @@ from tests.support.same_end import (
 )
 from zkprov.model.config.zoo_cfg import POINTER, SUPER_DIGEST
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.run_state import State
 from zkprov.plan.step_kinds import StepKind
 
@@ -100,7 +101,11 @@ def completion(commands: Sequence[Ended]) -> Ended | None:
             if outcome.events and outcome.name not in (*KEEP_MEMBERS, "resume"):
                 return None
             continue
-        if ended.end is not None:
+        # an adoption that was aborted may need a repair of zoo.cfg first, which is not its end
+        is_repaired_first = any(one.outcome.plan and one.outcome.plan.kind == PlanKind.REPAIR for one in commands[1:])
+        is_adoption = change.plan is not None and change.plan.kind == PlanKind.ADOPT
+        leads_on = is_adoption and is_repaired_first and outcome.name == "resume" and bool(outcome.commands)
+        if ended.end is not None and not leads_on:
             return ended
         own_runs |= runs
         if outcome.result is not None and outcome.result.state is State.UNDONE:

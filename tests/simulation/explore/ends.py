@@ -154,9 +154,10 @@ def _allowed_after_faults(end: End, hit: Collection[str], command: str, *, is_pl
             difference.name == "db.autocreate" and bool(hit) and command == "replace-node"
         ),
         "the hosts of a rebuild, which plans again without one that a fault has hit": lambda difference: (
-            bool(hit)
-            and command in REBUILDS
-            and difference.aspect in (Aspect.MEMBER, Aspect.SERVER, Aspect.BACKUP, Aspect.HOOK)
+            bool(hit) and command in REBUILDS and difference.aspect in (Aspect.MEMBER, Aspect.SERVER, Aspect.BACKUP)
+        ),
+        "the hooks of a rebuild that has left out such a host": lambda difference: (
+            command in REBUILDS and difference.aspect is Aspect.HOOK and not set(hit) <= end.members.keys()
         ),
         "the hooks of the newcomer period, if a new plan waits for a voter that the former one has added": lambda difference: (
             "-season" in difference.name and is_planned_again
